@@ -56,16 +56,17 @@ demo: $(if $(filter current,$(CLUSTER)),setup-quietly,setup-go)
 test:
 	@tests/run test
 
-## test-integration    Run the other tests, with plugins and a local control plane (requires Go and Chromium)
-.PHONY: test-integration
-test-integration: setup-go plugins
+## test-integration    Run the tests with plugins and a local control plane (requires Go and Chromium)
+## test-slow           Run the longest of those tests, which test-integration omits
+.PHONY: test-integration test-slow
+test-integration test-slow: setup-go plugins
 	@command -v promtool >/dev/null || tests/get-promtool "$(TOOLS)-prometheus/bin"
-	@tests/run test-integration
+	@tests/run $@
 
-## test-all            Run both suites with every injected failure instead of a sample, and with more generated scenarios
+## test-all            Run all three suites with every injected failure instead of a sample, and with more generated scenarios
 .PHONY: test-all
 test-all:
-	@CHAIN_TEST_SAMPLE=all CHAIN_TEST_SEEDS=0-26,35,1000000-1000007,1000030,2000000-2000002,3000000-3000002,4000000-4000008,5000000-5000009 CHAIN_TEST_STEPS=20 $(MAKE) --no-print-directory --keep-going test test-integration
+	@CHAIN_TEST_SAMPLE=all CHAIN_TEST_SEEDS=0-26,35,1000000-1000007,1000030,2000000-2000002,3000000-3000002,4000000-4000008,5000000-5000009 CHAIN_TEST_STEPS=20 $(MAKE) --no-print-directory --keep-going test test-integration test-slow
 
 ## test-real           Run both test suites with real nodes; see docs/contributing/testing.md
 .PHONY: test-real

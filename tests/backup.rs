@@ -140,7 +140,7 @@ fn run(of: &Operator, words: &[String]) -> (Option<i32>, String) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_page_moves_a_chain_to_another_cluster() {
+async fn slow_the_page_moves_a_chain_to_another_cluster() {
     let (second, here) = (second_plane(), volumes(plane()));
     let there = volumes(second);
     let home = Operator::new(plane(), "saved").await;

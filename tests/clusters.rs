@@ -73,7 +73,7 @@ async fn names(of: &Operator, group: &str, kind: &str) -> Vec<String> {
 const NODE_PORT: fn() -> Value = || json!({"type": "NodePort"});
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_chain_lives_in_two_clusters_by_one_file() {
+async fn slow_a_chain_lives_in_two_clusters_by_one_file() {
     let second = second_plane();
     let two = Two::new(second, "wide").await;
     let (home, west) = (&two.home, &two.west);
@@ -257,7 +257,7 @@ async fn signpost(of: &Operator, name: &str) -> Option<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_place_that_is_anothers_is_refused_before_anything_is_written() {
+async fn slow_a_place_that_is_anothers_is_refused_before_anything_is_written() {
     let second = second_plane();
     let two = Two::new(second, "taken").await;
     let (home, west) = (&two.home, &two.west);
@@ -370,7 +370,7 @@ async fn what_cannot_be_reached_or_is_another_is_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_that_stopped_between_services_and_all_else_is_finished() {
+async fn slow_a_run_that_stopped_between_services_and_all_else_is_finished() {
     let second = second_plane();
     // Crash the command at a sample of its first 18 crash points. They cover the writes of the state ConfigMap, the reference ConfigMap,
     // the Services in both clusters, the addresses, and some later objects.

@@ -21,7 +21,7 @@ jobs:
   check:
     # This image includes Go, kubectl, Google Chrome, and conda, which installs the linters.
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@v7
         with:
@@ -46,6 +46,7 @@ jobs:
         run: sudo ln -sf /usr/bin/google-chrome /usr/bin/chromium
       - run: sudo apt-get update -qq && sudo apt-get install -qq busybox
       - run: .ci/run
+      - run: make test-slow
       - run: make vet
       - run: make test-js
       - run: make test-publish

@@ -80,7 +80,7 @@ async fn the_backup_has_the_volume_as_it_was_at_the_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_rule_or_a_deleted_checkpoint_never_reaches_the_backup() {
+async fn slow_a_wrong_rule_or_a_deleted_checkpoint_never_reaches_the_backup() {
     for (name, work, reason, expected) in [
         (
             "changed-link",

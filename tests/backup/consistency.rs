@@ -24,7 +24,7 @@ pub async fn running(operator: &Operator) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_forms_no_quorum_without_the_newest_copy() {
+async fn slow_a_restore_forms_no_quorum_without_the_newest_copy() {
     let store = volumes(plane());
     let home = Operator::new(plane(), "newest").await;
     write_keys(&home);
@@ -88,7 +88,7 @@ async fn a_restore_forms_no_quorum_without_the_newest_copy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bft_orderers_get_the_newest_ledger_without_its_votes() {
+async fn slow_bft_orderers_get_the_newest_ledger_without_its_votes() {
     let store = volumes(plane());
     let home = Operator::new(plane(), "bft").await;
     write_keys(&home);
@@ -215,7 +215,7 @@ pub(super) fn replace_tar(pod: &Path, script: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_does_not_recover_discards_only_an_incomplete_backup() {
+async fn slow_a_node_that_does_not_recover_discards_only_an_incomplete_backup() {
     let store = volumes(plane());
     for (name, node, flags, is_complete) in [
         ("first", 0, "--allow-quorum-loss", false),
@@ -350,7 +350,7 @@ async fn a_minimal_backup_copies_the_member_and_restores_all_without_its_key() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_with_a_truncated_copy_stays_stopped() {
+async fn slow_a_node_with_a_truncated_copy_stays_stopped() {
     let store = volumes(plane());
     let home = Operator::new(plane(), "incomplete").await;
     write_keys(&home);

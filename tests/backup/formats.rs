@@ -26,7 +26,7 @@ async fn a_backup_in_format_1_is_restored_with_its_volumes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stopped_nodes_that_are_copied_in_parallel_get_their_own_data_back() {
+async fn slow_stopped_nodes_that_are_copied_in_parallel_get_their_own_data_back() {
     let store = volumes(plane());
     let user = Operator::new(plane(), "format-2").await;
     write_keys(&user);

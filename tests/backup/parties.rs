@@ -173,7 +173,7 @@ fn check_health_reports(alpha: &Alpha) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restored_quorum_starts_only_when_no_other_party_is_ahead() {
+async fn slow_a_restored_quorum_starts_only_when_no_other_party_is_ahead() {
     let alpha = Alpha::new("ahead").await;
     let user = &alpha.user;
     user.run("stop q --all --allow-quorum-loss");

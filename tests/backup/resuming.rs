@@ -75,7 +75,7 @@ impl Relay {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ten_drops_within_one_file_repeat_few_bytes() {
+async fn slow_ten_drops_within_one_file_repeat_few_bytes() {
     let store = volumes(plane());
     let user = Operator::new(plane(), "drops").await;
     write_keys(&user);

@@ -83,7 +83,7 @@ async fn password(user: &Operator) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_job_runs_again_when_an_option_changes_and_replicas_survive_a_stop() {
+async fn slow_a_job_runs_again_when_an_option_changes_and_replicas_survive_a_stop() {
     let user = with_cache("addon-job", "").await;
     let (first, _) = job(&user).await;
     user.run("apply demo").assert_lines_end_with(" unchanged");

@@ -306,7 +306,7 @@ async fn join_of_a_new_chain_stopped_at_each_write_is_finished_by_a_second_run()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_party_taken_in_or_out_at_each_write_is_finished_by_a_second_run() {
+async fn slow_a_party_taken_in_or_out_at_each_write_is_finished_by_a_second_run() {
     let bundles = Bundles::made().await;
     let join = format!("join -f {} --chain crash", bundles.second);
     let leave = "join --remove second --chain crash";

@@ -57,7 +57,7 @@ async fn age_default_image(user: &Operator, place: &str, image: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_derived_plugin_renders_the_objects_of_its_base() {
+async fn slow_every_derived_plugin_renders_the_objects_of_its_base() {
     let catalog = Catalog::built_in().unwrap();
     let bases = bases(&catalog);
     assert!(bases.len() > 30);
@@ -81,7 +81,7 @@ async fn every_derived_plugin_renders_the_objects_of_its_base() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_derived_plugin_behaves_like_its_base() {
+async fn slow_a_derived_plugin_behaves_like_its_base() {
     let catalog = Catalog::built_in().unwrap();
     let (bases, besu) = (bases(&catalog), catalog.known("besu").unwrap());
     let sizes = regex::Regex::new(r"[\d.]+ ?(\w?i?B|m?s)\b").unwrap();

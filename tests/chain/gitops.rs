@@ -188,7 +188,7 @@ impl Synced {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_read_a_synced_chain_and_refuse_to_change_it() {
+async fn slow_commands_read_a_synced_chain_and_refuse_to_change_it() {
     for manager in [ARGO_CD, FLUX] {
         let chain = Synced::new("read", manager).await;
         let tool = &chain.tool;

@@ -209,7 +209,7 @@ async fn chains_are_listed_selected_and_described() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stop_start_and_set_image_can_wait() {
+async fn slow_stop_start_and_set_image_can_wait() {
     let admin = plane().namespace("habits-stop").await;
     let tool = Tool::new(&admin.namespace);
     tool.run(&format!("create a {SMALL} --wait"));

@@ -13,7 +13,7 @@ fn rows(tool: &Tool, chain: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_is_seen_before_remembered_after_and_taken_back() {
+async fn slow_a_change_is_seen_before_remembered_after_and_taken_back() {
     let admin = plane().namespace("back").await;
     let tool = Tool::new(&admin.namespace);
     tool.run("create back --nodes 2 --expose-type ClusterIP --wait");

@@ -183,21 +183,21 @@ fn cases() -> Vec<(&'static str, &'static str)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_string_of_a_descriptor_or_a_phase_reaches_the_workstation() {
+async fn slow_no_string_of_a_descriptor_or_a_phase_reaches_the_workstation() {
     for (plugin, marker) in cases() {
         mark_phases(plugin, marker).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_string_of_an_operation_reaches_the_workstation() {
+async fn slow_no_string_of_an_operation_reaches_the_workstation() {
     for (plugin, marker) in cases() {
         mark_operations(plugin, marker).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_command_works_without_a_marker() {
+async fn slow_every_command_works_without_a_marker() {
     let user = Workstation::new().await;
     user.reset(&Plugins::new(user.namespace()));
     user.install();

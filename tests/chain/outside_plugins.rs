@@ -39,7 +39,7 @@ async fn what_get_prints_of_a_chain_with_installed_plugins_is_applied() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_names_of_a_stack_win_over_those_of_the_host() {
+async fn slow_the_names_of_a_stack_win_over_those_of_the_host() {
     // This stack uses names that the host also uses: the spec field `addons`, the kind `addon`, and the roles `addon` and `platform`.
     let user = crate::support::operator::Operator::new(plane(), "shoal").await;
     for name in ["pebble", "pebble_talker", "pebble_chorus"] {

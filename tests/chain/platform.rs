@@ -47,7 +47,7 @@ fn fields(user: &Operator, kind: &str, path: &str) -> String {
 
 /// All steps run in one test with a separate control plane, because CRDs and node labels would affect all other tests.
 #[tokio::test(flavor = "multi_thread")]
-async fn chains_adapt_to_the_cluster() {
+async fn slow_chains_adapt_to_the_cluster() {
     with_own_plane("platform", async |plane| {
         http_routes(plane).await;
         passthrough_routes(plane).await;

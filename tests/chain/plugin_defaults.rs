@@ -21,7 +21,7 @@ pub fn stored_addon(user: &Operator) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upgrade_takes_new_defaults_also_after_an_export_and_a_rollback() {
+async fn slow_an_upgrade_takes_new_defaults_also_after_an_export_and_a_rollback() {
     let user = with_cache("defaults-upgrade", "").await;
     user.write_file("chain.yaml", &user.run("get demo -o yaml"));
     user.run("apply -f chain.yaml");
@@ -103,7 +103,7 @@ async fn doctor_warns_about_a_vulnerable_image_until_its_hint_is_followed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_binary_keeps_the_image_of_a_node_until_the_user_accepts_the_new_one() {
+async fn slow_a_new_binary_keeps_the_image_of_a_node_until_the_user_accepts_the_new_one() {
     use chain_model::state::Store as _;
     use chain_model::state::revision::Setting;
 

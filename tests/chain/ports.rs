@@ -32,7 +32,7 @@ async fn node_ports(connection: &Connection) -> BTreeSet<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_chain_of_a_cluster_has_node_ports_of_its_own_for_good() {
+async fn slow_each_chain_of_a_cluster_has_node_ports_of_its_own_for_good() {
     let _usual = USUAL_PORTS.lock().await;
     let (one, two) = (
         plane().namespace("port-a").await,
@@ -148,7 +148,7 @@ fn both(tools: &[Tool; 2], line: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_that_are_made_at_once_share_neither_ports_nor_an_id() {
+async fn slow_two_that_are_made_at_once_share_neither_ports_nor_an_id() {
     let _usual = USUAL_PORTS.lock().await;
     let places = [
         plane().namespace("staging").await,

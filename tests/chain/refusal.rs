@@ -138,7 +138,7 @@ fn no_cluster_and_no_context_are_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_privileged_patch_needs_its_grant_until_the_live_objects_have_the_field() {
+async fn slow_a_privileged_patch_needs_its_grant_until_the_live_objects_have_the_field() {
     let user = crate::support::operator::Operator::new(plane(), "patch-grant").await;
     let write = |pod: &str| {
         let patch = format!(

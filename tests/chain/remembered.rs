@@ -98,7 +98,7 @@ async fn a_slip_of_the_hand_founds_no_chain() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn labels_stay_and_an_old_file_stops_and_starts_nobody() {
+async fn slow_labels_stay_and_an_old_file_stops_and_starts_nobody() {
     let admin = plane().namespace("labels").await;
     let tool = Tool::new(&admin.namespace);
     let file = tool.path("chain.yaml");

@@ -9,7 +9,7 @@ fn history(tool: &Tool) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stop_start_and_a_grown_volume_do_not_get_in_the_way() {
+async fn slow_stop_start_and_a_grown_volume_do_not_get_in_the_way() {
     let admin = plane().namespace("undo").await;
     let tool = Tool::new(&admin.namespace);
     tool.run("create undo --nodes 1 --expose-type ClusterIP --storage-size 1Gi --wait");

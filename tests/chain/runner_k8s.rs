@@ -57,7 +57,7 @@ async fn start_original(name: &str, first_port: u64) -> Operator {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_services_keep_their_addresses_while_a_node_moves_and_returns() {
+async fn slow_the_services_keep_their_addresses_while_a_node_moves_and_returns() {
     let user = start_original("runner", 32600).await;
     let address = || {
         user.kubectl(

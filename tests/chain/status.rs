@@ -190,7 +190,7 @@ async fn a_node_that_does_not_answer_fails_the_probe_in_few_words() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_image_that_is_not_there_is_named_while_it_is_waited_for() {
+async fn slow_an_image_that_is_not_there_is_named_while_it_is_waited_for() {
     let admin = plane().namespace("image").await;
     let tool = Tool::new(&admin.namespace);
     let file = tool.path("chain.yaml");

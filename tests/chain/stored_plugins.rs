@@ -22,7 +22,7 @@ fn teammate(user: &Operator) -> Operator {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_teammate_operates_restores_and_upgrades_a_chain_with_an_addon() {
+async fn slow_a_teammate_operates_restores_and_upgrades_a_chain_with_an_addon() {
     let author = with_cache("stored-addon", "--wait").await;
     let user = teammate(&author);
     for line in [
@@ -159,7 +159,7 @@ async fn a_build_above_the_limit_needs_a_source() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_preview_stores_no_grant_and_a_name_never_downgrades() {
+async fn slow_a_preview_stores_no_grant_and_a_name_never_downgrades() {
     let author = Operator::new(plane(), "stored-older").await;
     install_cache(&author, &VERSION_2);
     author.run("create demo --stack quorum --nodes 1 --addon cache --wait");

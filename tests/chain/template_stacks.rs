@@ -73,7 +73,7 @@ fn route(user: &Operator, servers: Vec<Server>, port: u16) -> tokio::task::JoinH
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_declared_requests_feed_every_check() {
+async fn slow_the_declared_requests_feed_every_check() {
     let user = Operator::new(plane(), "template-stack").await;
     let network = Arc::new(Mutex::new(Network::default()));
     let mut servers = Vec::new();

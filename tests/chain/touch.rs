@@ -77,7 +77,7 @@ async fn a_node_is_reached_by_its_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restart_replaces_pods_and_changes_nothing() {
+async fn slow_a_restart_replaces_pods_and_changes_nothing() {
     let admin = plane().namespace("again").await;
     let tool = Tool::new(&admin.namespace);
     tool.run("create again --nodes 3 --expose-type ClusterIP --wait");

@@ -136,7 +136,7 @@ async fn the_picture_is_the_same_for_other_tools() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_takes_what_metrics_prints() {
+async fn slow_a_server_takes_what_metrics_prints() {
     let one = Operator::new(plane(), "metrics").await;
     one.run("create tide --stack quorum --nodes 2 --client-metrics --expose-type ClusterIP");
     let (_, manifests, said) = one.output("metrics tide --scrape annotations --label team=sea");
@@ -223,7 +223,7 @@ async fn record_event(one: &Operator) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
+async fn slow_a_chain_is_looked_at_in_a_browser_by_keyboard_and_on_a_phone() {
     let one = quorum("browser").await;
     record_event(&one).await;
     let page = Dashboard::start(&one);

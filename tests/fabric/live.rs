@@ -70,7 +70,7 @@ fn words(all: &[&str]) -> BTreeSet<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_command_ends_with_a_chaincode_that_answers() {
+async fn slow_one_command_ends_with_a_chaincode_that_answers() {
     let front = Front::of(plane(), "live");
     let one = Operator::new(plane(), "fabriclive").await;
     let create = "create live --stack fabric --orgs lva,lvb --orderer-org lvo --peers 2 --orderers 3 \

@@ -175,7 +175,7 @@ async fn picture(of: &Operator, namespaces: &[&str]) -> BTreeSet<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
+async fn slow_a_run_that_stopped_among_the_places_is_finished_by_the_next() {
     let line = |prefix: &str| {
         format!(
             "create net --stack fabric --orgs {prefix}p --orderer-org {prefix}o --peers 1 --orderers 1"
@@ -268,7 +268,7 @@ async fn a_run_that_stopped_among_the_places_is_finished_by_the_next() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_organization_lives_in_a_namespace_of_its_own() {
+async fn slow_each_organization_lives_in_a_namespace_of_its_own() {
     let one = Operator::new(plane(), "fabrichome").await;
     let spec = "--stack fabric --orgs nsa,nsb --orderer-org nso --peers 1";
     one.run(&format!("create net {spec} --dry-run=server"));

@@ -135,7 +135,7 @@ fn add_and_remove_orderer(alpha: &Operator, beta: &Operator) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() {
+async fn slow_a_second_party_comes_into_the_channel_and_signs_in_a_home_of_its_own() {
     let front = Front::of(plane(), "pair");
     let (alpha, beta) = (
         Operator::new(plane(), "fabricalpha").await,

@@ -92,7 +92,7 @@ async fn lossy(chain: &str, requests: usize) -> Picture {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_network_whose_run_is_stopped_is_finished_by_the_next() {
+async fn slow_a_network_whose_run_is_stopped_is_finished_by_the_next() {
     let (wanted, requests, writes) = whole("stop").await;
     assert_eq!(lossy("stoplossy", requests).await, wanted);
     let stops = [

@@ -8,7 +8,7 @@ use super::plane::plane;
 use crate::support::pages;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_guide_leads_to_a_shared_transaction() {
+async fn slow_the_guide_leads_to_a_shared_transaction() {
     let front = Front::of(plane(), "trade");
     let (alpha, beta) = (
         Operator::new(plane(), "guidealpha").await,

@@ -33,7 +33,7 @@ fn sequences(front: &Front) -> Vec<i64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn apply_completes_an_upgrade_and_rollback_reverts_it() {
+async fn slow_apply_completes_an_upgrade_and_rollback_reverts_it() {
     let front = Front::of(plane(), "up");
     let operator = Operator::new(plane(), "fabricupgrade").await;
     let write = |chaincode: &str| operator.write_file("chain.yaml", &chain_file("up", chaincode));

@@ -104,7 +104,7 @@ fn the_commands_of_the_template_guide_lead_to_a_pushed_plugin() {
 }
 
 #[test]
-fn the_commands_of_the_guide_lead_to_an_installed_plugin() {
+fn slow_the_commands_of_the_guide_lead_to_an_installed_plugin() {
     let (home, ran) = follow("docs/guides/write-a-plugin.md", None);
     assert!(ran >= 15, "only {ran} commands were found");
     let data = home.path().join(".local/share/kubectl-chain/plugins");
@@ -140,7 +140,7 @@ fn the_stack_guide_runs_and_quotes_the_sample() {
 }
 
 #[test]
-fn the_rust_stack_guide_runs_and_quotes_the_generated_project() {
+fn slow_the_rust_stack_guide_runs_and_quotes_the_generated_project() {
     let (page, project) = (
         "docs/guides/write-a-stack-in-rust.md",
         super::stacks::built(),

@@ -54,7 +54,7 @@ fn plugin(name: &str) -> String {
 }
 
 #[test]
-fn new_projects_pass_their_tests_without_a_warning() {
+fn slow_new_projects_pass_their_tests_without_a_warning() {
     let mut cargo = std::process::Command::new("cargo");
     cargo
         .args(["test", "--workspace", "--lib"])

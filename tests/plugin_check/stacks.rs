@@ -56,7 +56,7 @@ fn render(user: &User, spec: &Value) -> (String, String) {
 }
 
 #[test]
-fn a_new_stack_passes_its_tests_and_its_check() {
+fn slow_a_new_stack_passes_its_tests_and_its_check() {
     let mut cargo = std::process::Command::new("cargo");
     cargo
         .args(["test", "--lib"])

@@ -82,7 +82,7 @@ async fn a_party_is_known_by_its_id_and_its_bundles_have_an_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn besu_refuses_a_removed_party_until_it_joins_again() {
+async fn slow_besu_refuses_a_removed_party_until_it_joins_again() {
     let alpha = Operator::new(plane(), "ban-a").await;
     let beta = Operator::new(plane(), "ban-b").await;
     alpha

@@ -37,7 +37,7 @@ fn texts(list: &Value, kind: &str) -> Vec<String> {
 }
 
 #[test]
-fn another_client_is_driven_by_the_same_consensus() {
+fn slow_another_client_is_driven_by_the_same_consensus() {
     let home = tempfile::tempdir().unwrap();
     let client = plain_client(home.path());
     // Istanbul and QBFT identify a validator by its node key, and Clique by its account.

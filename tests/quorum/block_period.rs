@@ -24,7 +24,7 @@ async fn periods(user: &Operator) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_new_besu_chain_with_qbft_gets_short_blocks() {
+async fn slow_only_a_new_besu_chain_with_qbft_gets_short_blocks() {
     for (flags, expected) in [
         ("evm --consensus-empty-block-period 60", json!([1, 60])),
         ("evm --consensus-block-period 5", json!([5, null])),

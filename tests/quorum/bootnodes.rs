@@ -106,7 +106,7 @@ async fn parties_may_use_related_stacks_but_not_different_clients() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_chains_join_with_the_files_of_other_tools() {
+async fn slow_two_chains_join_with_the_files_of_other_tools() {
     for stack in ["evm", "quorum"] {
         let alpha = Operator::new(plane(), &format!("lists-alpha-{stack}")).await;
         let beta = Operator::new(plane(), &format!("lists-beta-{stack}")).await;

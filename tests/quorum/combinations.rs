@@ -5,7 +5,7 @@ use super::Operator;
 use super::plane::plane;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_combination_is_taken_strictly_by_the_server() {
+async fn slow_every_combination_is_taken_strictly_by_the_server() {
     let one = Operator::new(plane(), "mix").await;
     let mut count = 0;
     for consensus in ["istanbul", "qbft", "raft", "clique"] {

@@ -153,7 +153,7 @@ fn naming(place: &str) -> String {
 }
 
 #[test]
-fn folders_of_keys_that_are_there_are_kept() {
+fn slow_folders_of_keys_that_are_there_are_kept() {
     let usual = ["out/config/key1", "out/config/key2"];
     let older = "UTC--2020-03-09T14-22-05.118200417Z--22ba3986629768ed98eee8dcfc044ab719c07ba8";
     for (file, folders, account) in [

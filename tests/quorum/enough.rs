@@ -32,7 +32,7 @@ async fn may_go(one: &Operator, name: &str, wanted: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_leaves_too_few_validators_is_refused_with_the_arithmetic_and_the_way() {
+async fn slow_what_leaves_too_few_validators_is_refused_with_the_arithmetic_and_the_way() {
     let one = Operator::new(plane(), "enough").await;
     one.run("create r --stack quorum --consensus qbft --nodes 4 --wait");
     let spec = budget(&one, "r-validators").await;
@@ -137,7 +137,7 @@ async fn the_chain_itself_says_who_votes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_agree_about_a_lost_quorum_and_a_bad_image() {
+async fn slow_commands_agree_about_a_lost_quorum_and_a_bad_image() {
     let user = Operator::new(plane(), "agree").await;
     user.run("create t --stack quorum --consensus qbft --nodes 4 --expose-type ClusterIP --wait");
     let (code, _, notes) = user.output("apply t --nodes 2 --dry-run");

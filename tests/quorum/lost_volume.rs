@@ -20,7 +20,7 @@ async fn lose_volumes(operator: &Operator, workload: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lost_private_state_is_reported_until_the_user_accepts_the_loss() {
+async fn slow_lost_private_state_is_reported_until_the_user_accepts_the_loss() {
     let one = Operator::new(plane(), "lost").await;
     one.run("create p --stack quorum --consensus qbft --nodes 2 --privacy tessera --wait");
     lose_volumes(&one, "p-node1").await;
@@ -63,7 +63,7 @@ async fn lost_private_state_is_reported_until_the_user_accepts_the_loss() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_terminating_pod_is_no_running_voter() {
+async fn slow_a_terminating_pod_is_no_running_voter() {
     let one = Operator::new(plane(), "dying").await;
     one.run("create t --stack quorum --consensus qbft --nodes 4 --wait");
     let finalizers = |list: &str| {

@@ -27,7 +27,7 @@ fn fingerprint(said: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn parties_join_each_other_by_one_file_each_way() {
+async fn slow_parties_join_each_other_by_one_file_each_way() {
     let second = second_plane();
     let (alpha, beta) = (
         Operator::new(plane(), "alpha").await,
@@ -341,7 +341,7 @@ fn hosted(consensus: &str, host: &str, more: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn parties_of_qbft_join_and_endpoints_tell_what_the_server_assigned() {
+async fn slow_parties_of_qbft_join_and_endpoints_tell_what_the_server_assigned() {
     let second = second_plane();
     let (alpha, beta) = (
         Operator::new(plane(), "qalpha").await,

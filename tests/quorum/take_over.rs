@@ -47,7 +47,7 @@ fn bind_volumes(one: &Operator) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_network_moves_node_by_node_and_back() {
+async fn slow_a_network_moves_node_by_node_and_back() {
     let pods = plane().pods_folder();
     let one = Operator::new(plane(), "moves").await;
     let objects = one.home.path().join("objects.yaml");
@@ -161,7 +161,7 @@ async fn a_network_moves_node_by_node_and_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_helm_installation_of_besu_keeps_its_volumes_and_services() {
+async fn slow_a_helm_installation_of_besu_keeps_its_volumes_and_services() {
     let (pods, one) = (plane().pods_folder(), Operator::new(plane(), "chart").await);
     let apply = |text: &str| {
         one.write_file("objects.yaml", text);

@@ -21,7 +21,7 @@ async fn read(one: &Operator) -> (Value, Value) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() {
+async fn slow_a_transition_ahead_restarts_the_nodes_and_one_in_the_past_is_refused() {
     let pods = plane().pods_folder();
     let one = Operator::new(plane(), "later").await;
     let chain = |transitions: &str| {

@@ -13,7 +13,7 @@ const KEYS: [&str; 2] = [
 ];
 
 #[test]
-fn an_erased_key_is_in_no_secret_and_no_rollback_selects_it() {
+fn slow_an_erased_key_is_in_no_secret_and_no_rollback_selects_it() {
     for chain in ["besu", "goquorum"] {
         let mut world = World::new(Chain::find(chain));
         world
@@ -36,7 +36,7 @@ fn an_erased_key_is_in_no_secret_and_no_rollback_selects_it() {
 }
 
 #[test]
-fn the_erasure_survives_a_kill_at_each_write() {
+fn slow_the_erasure_survives_a_kill_at_each_write() {
     let points: Vec<usize> = (1..=24).collect();
     let mut world = World::new(Chain::find("goquorum"));
     for (number, point) in chain_rehearsal::sample(&points, 3).into_iter().enumerate() {
@@ -51,7 +51,7 @@ fn the_erasure_survives_a_kill_at_each_write() {
 }
 
 #[test]
-fn rotate_switches_to_the_external_key_that_the_user_names() {
+fn slow_rotate_switches_to_the_external_key_that_the_user_names() {
     let mut world = World::new(Chain::find("besu"));
     let rotate = |key: &str, file: &str| {
         format!(

@@ -473,7 +473,7 @@ fn run_and_print(title: &str, mut scenario: Scenario) -> Report {
 }
 
 #[test]
-fn generated_scenarios_keep_the_invariants() {
+fn slow_generated_scenarios_keep_the_invariants() {
     let queue = Mutex::new(selected().into_iter());
     let work = || {
         let scenarios = std::iter::from_fn(|| queue.lock().unwrap().next());

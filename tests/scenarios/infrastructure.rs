@@ -46,7 +46,7 @@ impl World {
 }
 
 #[test]
-fn rebalancing_restores_the_fault_tolerance_after_a_drain() {
+fn slow_rebalancing_restores_the_fault_tolerance_after_a_drain() {
     let mut world = World::new(Chain::find("besu"));
     let safe = "fault tolerance: 1 voter\n  survives the loss of any Kubernetes node\n  survives the loss of any zone";
     world.expect("status", &[0]).assert_contains(safe);
@@ -121,7 +121,7 @@ fn a_pod_is_replaced_only_when_its_kubernetes_node_is_known_to_be_off() {
 }
 
 #[test]
-fn the_hint_for_a_dead_kubernetes_node_also_replaces_the_pod_of_an_addon() {
+fn slow_the_hint_for_a_dead_kubernetes_node_also_replaces_the_pod_of_an_addon() {
     let mut world = World::new(Chain::find("goquorum"));
     let host = world.host_of("gateway");
     world.set_power(&host, false);
@@ -139,7 +139,7 @@ fn the_hint_for_a_dead_kubernetes_node_also_replaces_the_pod_of_an_addon() {
 }
 
 #[test]
-fn restore_spreads_local_volumes_and_repair_replaces_a_lost_one() {
+fn slow_restore_spreads_local_volumes_and_repair_replaces_a_lost_one() {
     let mut world = World::new(&LOCAL);
     for claim in world.now.claims.keys() {
         crate::support::guests::put(&plane_folder("store").join(claim).join("blocks"), b"blocks");
@@ -204,7 +204,7 @@ fn restore_spreads_local_volumes_and_repair_replaces_a_lost_one() {
 }
 
 #[test]
-fn after_a_scale_down_the_hint_is_to_wait_and_no_pvc_is_deleted() {
+fn slow_after_a_scale_down_the_hint_is_to_wait_and_no_pvc_is_deleted() {
     let mut world = World::new(&LOCAL);
     let before = world.now.claims.clone();
     let views = world.expect("scale-down", &[1, 1]);
@@ -221,7 +221,7 @@ fn after_a_scale_down_the_hint_is_to_wait_and_no_pvc_is_deleted() {
 }
 
 #[test]
-fn doctor_leads_from_a_full_volume_to_an_expanded_one() {
+fn slow_doctor_leads_from_a_full_volume_to_an_expanded_one() {
     let mut world = World::new(&LOCAL);
     let df = plane_folder("pods")
         .join(path_of(&world.now.pods["node1"]))

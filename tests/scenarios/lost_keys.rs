@@ -6,7 +6,7 @@ use super::chains::{Chain, TEMPLATE};
 use super::world::World;
 
 #[test]
-fn repair_recreates_the_key_secret_of_every_stack() {
+fn slow_repair_recreates_the_key_secret_of_every_stack() {
     let chains = ["besu", "goquorum", "cita", "fabric", "qr-22a52ba"].map(Chain::find);
     let chains: Vec<_> = chains.into_iter().chain([&TEMPLATE]).collect();
     for &chain in chain_rehearsal::sample(&chains, 3) {
@@ -19,7 +19,7 @@ fn repair_recreates_the_key_secret_of_every_stack() {
 }
 
 #[test]
-fn without_the_keys_the_rest_of_the_chain_is_saved_and_the_node_can_be_replaced() {
+fn slow_without_the_keys_the_rest_of_the_chain_is_saved_and_the_node_can_be_replaced() {
     let mut world = World::new(Chain::find("besu"));
     world.delete_keys("node3", false);
     for line in [

@@ -60,7 +60,7 @@ fn run_as(world: &mut World, user: &str, lines: &str) {
 }
 
 #[test]
-fn the_published_roles_cover_the_life_of_a_chain() {
+fn slow_the_published_roles_cover_the_life_of_a_chain() {
     let mut world = World::new(Chain::find("besu"));
     grant(&world, "viewer", &published("viewer"), "list pods");
     run_as(

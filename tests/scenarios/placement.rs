@@ -101,7 +101,7 @@ fn the_first_placement_spreads_and_a_pod_returns_during_a_zone_outage() {
 }
 
 #[test]
-fn required_constraints_refuse_a_restart_until_apply_removes_them() {
+fn slow_required_constraints_refuse_a_restart_until_apply_removes_them() {
     let mut world = World::new(&CONSTRAINED);
     let nodes = || world.now.pods.keys();
     let shares_host = |node: &&String| {

@@ -36,7 +36,7 @@ impl World {
 }
 
 #[test]
-fn stop_and_backup_do_not_spread_a_bad_image() {
+fn slow_stop_and_backup_do_not_spread_a_bad_image() {
     let mut world = start("fabric");
     world.expect("set image peer=example/neverready:test", &[1]);
     assert!(has_image(&world.now.template("peer0.org1"), BAD_IMAGE));
@@ -48,7 +48,7 @@ fn stop_and_backup_do_not_spread_a_bad_image() {
 }
 
 #[test]
-fn a_rollback_removes_a_new_variable() {
+fn slow_a_rollback_removes_a_new_variable() {
     let mut world = start("raft");
     for (step, is_set) in [("set-env client 1", true), ("rollback", false)] {
         world.expect(step, &[0]);
@@ -60,7 +60,7 @@ fn a_rollback_removes_a_new_variable() {
 }
 
 #[test]
-fn only_apply_rolls_out_the_output_of_a_new_binary() {
+fn slow_only_apply_rolls_out_the_output_of_a_new_binary() {
     let mut world = start("ev-3021653");
     for step in ["backup", "stop node3", "start node3", "restart node0"] {
         world.expect(step, &[0]);
@@ -85,7 +85,7 @@ fn an_operation_does_not_prune_the_peer_that_a_teammate_adds() {
 }
 
 #[test]
-fn an_operation_that_amends_twice_keeps_both_changes() {
+fn slow_an_operation_that_amends_twice_keeps_both_changes() {
     static KAFKA: Chain = created(
         "kafka",
         Stack::Fabric(Release::V1_4),
@@ -148,7 +148,7 @@ fn a_rollout_keeps_its_lock_while_it_waits() {
 }
 
 #[test]
-fn other_commands_are_refused_during_a_backup() {
+fn slow_other_commands_are_refused_during_a_backup() {
     let mut world = start("fabric");
     let line = "backup --as alice --as-group system:masters";
     let mut backup = Process::start(&world, line, &[("CHAIN_HOLD_AT", "1,after,POST,pod/")]);
@@ -170,7 +170,7 @@ fn other_commands_are_refused_during_a_backup() {
 }
 
 #[test]
-fn a_killed_backup_is_reported_and_cleaned_up() {
+fn slow_a_killed_backup_is_reported_and_cleaned_up() {
     let mut world = start("raft");
     for cleanup in ["doctor --fix", "restart node2"] {
         world.expect(&format!("kill {COPYING_BACKUP}"), &[]);
@@ -190,7 +190,7 @@ fn a_killed_backup_is_reported_and_cleaned_up() {
 }
 
 #[test]
-fn a_killed_backup_from_checkpoints_leaves_no_node_stopped() {
+fn slow_a_killed_backup_from_checkpoints_leaves_no_node_stopped() {
     let mut world = start("raft");
     world.expect("linked kill 1,after,PATCH,statefulset backup", &[]);
     assert_eq!(world.counts["signal"], 1);
@@ -214,7 +214,7 @@ fn a_backup_cleans_up_after_sighup() {
 }
 
 #[test]
-fn the_error_of_a_restart_that_timed_out_can_be_cleared() {
+fn slow_the_error_of_a_restart_that_timed_out_can_be_cleared() {
     let mut world = start("raft");
     for remedy in ["heal", "apply", "doctor --fix"] {
         world.expect("stall node1", &[1]);
@@ -232,7 +232,7 @@ fn an_upgrade_raises_the_minimum_version() {
 }
 
 #[test]
-fn unknown_state_fields_are_preserved() {
+fn slow_unknown_state_fields_are_preserved() {
     let mut world = start("raft");
     let mut head = world.now.head.clone();
     head["future"] = json!({"kept": true});
@@ -248,7 +248,7 @@ fn unknown_state_fields_are_preserved() {
 }
 
 #[test]
-fn a_takeover_cancels_the_former_holder() {
+fn slow_a_takeover_cancels_the_former_holder() {
     let mut world = start("raft");
     world.expect(
         &format!("hold {COPYING_BACKUP} / apply --force-unlock"),
@@ -259,7 +259,7 @@ fn a_takeover_cancels_the_former_holder() {
 }
 
 #[test]
-fn a_schedule_waits_for_a_backup() {
+fn slow_a_schedule_waits_for_a_backup() {
     let mut world = start("raft");
     world.expect(
         &format!("hold {COPYING_BACKUP} / run-schedule backup"),
@@ -269,7 +269,7 @@ fn a_schedule_waits_for_a_backup() {
 }
 
 #[test]
-fn queries_need_no_lock() {
+fn slow_queries_need_no_lock() {
     let mut world = start("raft");
     for query in [
         "run status node1",
@@ -290,7 +290,7 @@ fn replay(chain: &str, steps: &str) {
 }
 
 #[test]
-fn a_node_that_a_killed_command_only_announced_can_be_dropped_and_added() {
+fn slow_a_node_that_a_killed_command_only_announced_can_be_dropped_and_added() {
     replay(
         "raft",
         "kill 2,after,PUT scale --nodes 4; heal; scale --nodes 4",
@@ -298,7 +298,7 @@ fn a_node_that_a_killed_command_only_announced_can_be_dropped_and_added() {
 }
 
 #[test]
-fn doctor_advises_a_rollback_of_a_bad_image_that_reached_stopped_nodes() {
+fn slow_doctor_advises_a_rollback_of_a_bad_image_that_reached_stopped_nodes() {
     replay(
         "raft",
         "stop --all; set image client=example/neverready:24.4.1; heal",
@@ -306,7 +306,7 @@ fn doctor_advises_a_rollback_of_a_bad_image_that_reached_stopped_nodes() {
 }
 
 #[test]
-fn doctor_names_the_stopped_voter_that_blocks_its_remedy() {
+fn slow_doctor_names_the_stopped_voter_that_blocks_its_remedy() {
     replay("qr-22a52ba", "stop node0; apply; heal");
 }
 
@@ -329,7 +329,7 @@ fn a_former_holder_creates_no_temporary_pod() {
 }
 
 #[test]
-fn start_replaces_a_deleted_volume_and_names_the_repair() {
+fn slow_start_replaces_a_deleted_volume_and_names_the_repair() {
     let mut world = start("raft");
     world.expect("lose-volume node1", &[]);
     world.expect("stop node1", &[0]);
@@ -340,7 +340,7 @@ fn start_replaces_a_deleted_volume_and_names_the_repair() {
 }
 
 #[test]
-fn a_removal_that_is_killed_before_its_revision_keeps_the_node() {
+fn slow_a_removal_that_is_killed_before_its_revision_keeps_the_node() {
     replay(
         "cita",
         "scale --nodes 4; kill 2,after,PUT scale --nodes 3; heal; scale --nodes 3",
@@ -348,7 +348,7 @@ fn a_removal_that_is_killed_before_its_revision_keeps_the_node() {
 }
 
 #[test]
-fn a_stopped_chain_keeps_its_validators() {
+fn slow_a_stopped_chain_keeps_its_validators() {
     let mut world = start("besu");
     for step in [
         "scale --nodes 6",
@@ -367,7 +367,7 @@ fn a_stopped_chain_keeps_its_validators() {
 }
 
 #[test]
-fn an_upgrade_starts_a_repaired_raft_node_that_was_stopped() {
+fn slow_an_upgrade_starts_a_repaired_raft_node_that_was_stopped() {
     let mut world = start("qr-22a52ba");
     world.expect("lose-volume node1", &[]);
     world.expect("stop node1", &[0]);
@@ -383,7 +383,7 @@ fn an_upgrade_starts_a_repaired_raft_node_that_was_stopped() {
 }
 
 #[test]
-fn doctor_names_the_stopped_peer_for_which_a_hook_waits() {
+fn slow_doctor_names_the_stopped_peer_for_which_a_hook_waits() {
     let mut world = start("fabric");
     world.expect("stop peer1.org1", &[0]);
     world.expect("scale --peers 3 --timeout 3s", &[1]);
@@ -420,7 +420,7 @@ fn a_killed_consistent_backup_is_cleaned_up_and_a_complete_one_restores() {
 }
 
 #[test]
-fn a_peer_that_is_added_to_a_stopped_chain_joins_its_channel_at_the_start() {
+fn slow_a_peer_that_is_added_to_a_stopped_chain_joins_its_channel_at_the_start() {
     let mut world = start("fabric");
     for step in ["stop --all", "scale --peers 3", "start --all", "doctor"] {
         world.expect(step, &[0]);
@@ -448,7 +448,7 @@ fn plans_say_when_they_interrupt_commits() {
 }
 
 #[test]
-fn a_rotation_resumes_after_a_kill_and_blocks_only_related_keys() {
+fn slow_a_rotation_resumes_after_a_kill_and_blocks_only_related_keys() {
     let mut world = start("fabric");
     world
         .expect("rotate org1", &[1])
@@ -491,7 +491,7 @@ fn the_key_of_an_addon_is_replaced_without_a_hook() {
 }
 
 #[test]
-fn commands_work_on_objects_that_another_tool_recreated() {
+fn slow_commands_work_on_objects_that_another_tool_recreated() {
     let mut world = start("raft");
     world.expect("restart node0", &[0]);
     let pod = world.now.pod_uid("node0").cloned();
@@ -519,7 +519,7 @@ fn commands_work_on_objects_that_another_tool_recreated() {
 }
 
 #[test]
-fn a_minimal_backup_copies_a_node_that_agrees_with_the_voters() {
+fn slow_a_minimal_backup_copies_a_node_that_agrees_with_the_voters() {
     let mut world = start("besu");
     world.expect("scale --nodes 5", &[0]);
     let network = world.network();
@@ -556,6 +556,6 @@ fn a_minimal_backup_copies_a_node_that_agrees_with_the_voters() {
 }
 
 #[test]
-fn an_unfinished_rotation_first_starts_the_stopped_voter() {
+fn slow_an_unfinished_rotation_first_starts_the_stopped_voter() {
     replay("raft", "stop node2; rotate node0; heal");
 }

@@ -6,7 +6,7 @@ use super::chains::{Chain, FABRIC_APART};
 use super::world::World;
 
 #[test]
-fn restore_and_create_bring_back_the_records_of_running_nodes() {
+fn slow_restore_and_create_bring_back_the_records_of_running_nodes() {
     let mut world = World::new(&FABRIC_APART);
     for step in [
         "namespace 999 restore",
@@ -19,7 +19,7 @@ fn restore_and_create_bring_back_the_records_of_running_nodes() {
 }
 
 #[test]
-fn no_command_silently_reverts_what_is_newer_than_the_backup() {
+fn slow_no_command_silently_reverts_what_is_newer_than_the_backup() {
     let mut world = World::new(&FABRIC_APART);
     world.expect("backup", &[0]);
     world.expect("set image peer=example/newer:test", &[0]);
@@ -66,7 +66,7 @@ fn create_gives_no_new_keys_to_surviving_nodes() {
 }
 
 #[test]
-fn status_fails_without_the_state_and_restore_keeps_a_node_with_a_repaired_key() {
+fn slow_status_fails_without_the_state_and_restore_keeps_a_node_with_a_repaired_key() {
     let mut world = World::new(Chain::find("besu"));
     for step in ["backup", "scale --nodes 5"] {
         world.expect(step, &[0]);
@@ -102,7 +102,7 @@ fn status_fails_without_the_state_and_restore_keeps_a_node_with_a_repaired_key()
 }
 
 #[test]
-fn a_channel_that_is_newer_than_the_backup_is_named_and_never_created_again() {
+fn slow_a_channel_that_is_newer_than_the_backup_is_named_and_never_created_again() {
     let mut world = World::new(&FABRIC_APART);
     for line in [
         "backup --volumes none",

@@ -36,7 +36,7 @@ fn a_rotation_protects_the_validator_set_and_its_budget() {
 }
 
 #[test]
-fn a_rotation_keeps_its_node_stopped_without_changing_the_spec() {
+fn slow_a_rotation_keeps_its_node_stopped_without_changing_the_spec() {
     for (chain, node) in [("raft", "node1"), ("fabric", "orderer1.orderer")] {
         let mut world = World::new(Chain::find(chain));
         world.expect(&format!("kill {ACTIVATION} rotate {node}"), &[]);

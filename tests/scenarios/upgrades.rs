@@ -45,7 +45,7 @@ fn a_besu_upgrade_warns_and_its_rollback_is_refused_with_a_remedy() {
 }
 
 #[test]
-fn a_failed_besu_upgrade_is_rolled_back_only_if_it_has_not_started() {
+fn slow_a_failed_besu_upgrade_is_rolled_back_only_if_it_has_not_started() {
     let mut world = World::new(&BESU);
     let apply = |registry| {
         format!("apply --client-image {registry}/besu:26.11.2 --rollback-on-failure --timeout 10s")
@@ -101,7 +101,7 @@ fn a_besu_image_counts_only_if_its_node_has_started() {
 const LEGACY_FLAG: &str = "--Xbft-legacy-protocol-encoding";
 
 #[test]
-fn an_upgrade_across_the_bft_encoding_keeps_the_quorum_and_removes_its_flag() {
+fn slow_an_upgrade_across_the_bft_encoding_keeps_the_quorum_and_removes_its_flag() {
     let mut world = World::new(&OLD_BESU);
     let set = |tag| format!("set image client=hyperledger/besu:{tag}");
     let revision = world.now.head["revision"].clone();
@@ -129,7 +129,7 @@ fn an_upgrade_across_the_bft_encoding_keeps_the_quorum_and_removes_its_flag() {
 }
 
 #[test]
-fn a_validator_with_another_encoding_is_no_spare_voter() {
+fn slow_a_validator_with_another_encoding_is_no_spare_voter() {
     let mut world = World::new(&OLD_BESU);
     let nodes = "[{services: {client: {image: 'hyperledger/besu:26.5.0'}}}, {}, {}, {}]";
     let file = format!(

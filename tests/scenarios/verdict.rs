@@ -9,7 +9,7 @@ use super::{PLANE, RUNTIME, wait_until};
 use crate::support::operator::Operator;
 
 #[test]
-fn an_isolated_validator_is_not_spare_and_can_be_repaired() {
+fn slow_an_isolated_validator_is_not_spare_and_can_be_repaired() {
     let mut world = World::new(Chain::find("goquorum"));
     world.expect("isolate node2", &[]);
     world
@@ -31,7 +31,7 @@ fn an_isolated_validator_is_not_spare_and_can_be_repaired() {
 }
 
 #[test]
-fn the_flag_overrides_the_verdict_and_all_views_show_the_halt() {
+fn slow_the_flag_overrides_the_verdict_and_all_views_show_the_halt() {
     let mut world = World::new(Chain::find("cita"));
     world.expect("isolate node1", &[]);
     world
@@ -43,7 +43,7 @@ fn the_flag_overrides_the_verdict_and_all_views_show_the_halt() {
 }
 
 #[test]
-fn a_change_on_a_halted_chain_prints_the_cause_and_its_remedy() {
+fn slow_a_change_on_a_halted_chain_prints_the_cause_and_its_remedy() {
     let user = RUNTIME.block_on(Operator::new(&PLANE, "halted"));
     user.run("create halted --nodes 4 --wait");
     user.run("stop halted node1 node2 --allow-quorum-loss");
@@ -107,7 +107,7 @@ fn the_hint_for_a_fault_tolerance_of_zero_adds_the_missing_voters() {
 }
 
 #[test]
-fn the_scenarios_check_that_a_halt_is_explained() {
+fn slow_the_scenarios_check_that_a_halt_is_explained() {
     let mut world = World::new(Chain::find("besu"));
     world.expect("stop node1 node2 --allow-quorum-loss", &[0]);
     world.step("apply --expose-type NodePort").unwrap();

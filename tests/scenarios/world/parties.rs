@@ -504,7 +504,7 @@ fn a_fabric_party_keeps_its_keys_until_it_has_left_the_channel() {
 }
 
 #[test]
-fn the_network_follows_new_addresses_and_survives_a_cut_link() {
+fn slow_the_network_follows_new_addresses_and_survives_a_cut_link() {
     let mut parties = Parties::new(Chain::find("goquorum-parties"));
     for step in ["beta move", "gamma cut beta stop node0"] {
         parties
