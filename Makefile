@@ -113,9 +113,6 @@ lint: setup-quietly
 			actionlint cargo-deny=$(DENY_VERSION) oxlint ruff shellcheck ty; fi
 	@command -v cargo-deny >/dev/null || cargo install --locked --debug --root "$(TOOLS)" cargo-deny@$(DENY_VERSION)
 	cargo deny --locked check licenses bans sources
-	cargo clippy --workspace --all-targets -- -D warnings
-	cargo clippy --test cluster -- -D warnings
-	cargo clippy -p chain-plugin-sdk --no-default-features -- -D warnings
 	@if [[ -e sample-plugins/Cargo.toml ]]; then \
 		set -x; cargo fmt --manifest-path sample-plugins/Cargo.toml --all --check; fi
 	$(call if_installed,gofmt,files=$$(gofmt -l tests packaging) && [[ -z $$files ]])
@@ -128,6 +125,9 @@ lint: setup-quietly
 		$$(find crates plugins tests/real/contracts -name "*.sh" -not -path "*/node_modules/*"))
 	$(call if_installed,actionlint,actionlint .github/workflows/*.yml && \
 		sed -n '/^name: test$$/$(COMMA)/^```/p' docs/guides/ci.md | sed '$$d; s|OWNER/REPOSITORY@.*|./|' | actionlint -stdin-filename .github/workflows/ci.yml -)
+	cargo clippy --workspace --all-targets -- -D warnings
+	cargo clippy --test cluster -- -D warnings
+	cargo clippy -p chain-plugin-sdk --no-default-features -- -D warnings
 	@echo 'make lint: clean'
 
 ## vet                 Run go vet on all Go modules; slower than in `make lint`, because it compiles Kubernetes
