@@ -102,7 +102,7 @@ impl Alpha {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_name_the_absent_validator_of_another_party() {
+async fn slow_commands_name_the_absent_validator_of_another_party() {
     let alpha = Alpha::new("absent").await;
     let user = &alpha.user;
     for line in [

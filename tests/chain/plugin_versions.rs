@@ -105,7 +105,7 @@ fn assert_has(printed: &str, parts: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_chain_uses_its_recorded_build_until_an_upgrade_is_accepted() {
+async fn slow_a_chain_uses_its_recorded_build_until_an_upgrade_is_accepted() {
     let user = User::new("versions-update").await;
     user.install_samples("0.9.0");
     user.run(&format!("{CREATE} --wait"));

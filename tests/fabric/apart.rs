@@ -27,7 +27,7 @@ spec:
 ";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_peer_in_another_cluster_gets_blocks_by_the_address_outside() {
+async fn slow_a_peer_in_another_cluster_gets_blocks_by_the_address_outside() {
     let front = Front::of(plane(), "far");
     front.is_apart(&[
         ("farorder", "alpha"),

@@ -12,7 +12,7 @@ const DIGEST: &str = "registry.example/basic@sha256:\
     aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_combination_is_taken_strictly_by_the_server() {
+async fn slow_every_combination_is_taken_strictly_by_the_server() {
     let one = Operator::new(plane(), "fabricmix").await;
     let mut lines = Vec::new();
     let orderers = [

@@ -74,7 +74,7 @@ fn slow_new_projects_pass_their_tests_without_a_warning() {
 }
 
 #[test]
-fn new_projects_pass_their_check() {
+fn slow_new_projects_pass_their_check() {
     let user = User::new();
     for (name, ..) in PROJECTS {
         let out = user.run(&format!("plugin check {}", plugin(name)));
@@ -119,7 +119,7 @@ fn a_project_is_begun_in_a_new_place_and_with_words_that_there_are() {
 }
 
 #[test]
-fn an_input_that_is_printed_makes_the_call() {
+fn slow_an_input_that_is_printed_makes_the_call() {
     let user = User::new();
     let own = plugin("my_storage");
     for (plugin, call) in [
@@ -159,7 +159,7 @@ fn an_input_that_is_printed_makes_the_call() {
 }
 
 #[test]
-fn what_a_plugin_renders_is_held_against_what_it_rendered_before() {
+fn slow_what_a_plugin_renders_is_held_against_what_it_rendered_before() {
     let user = User::new();
     user.write(
         "my_storage.wasm",
@@ -194,7 +194,7 @@ fn what_a_plugin_renders_is_held_against_what_it_rendered_before() {
 }
 
 #[test]
-fn a_component_from_elsewhere_becomes_a_plugin() {
+fn slow_a_component_from_elsewhere_becomes_a_plugin() {
     let user = User::new();
     let component = std::fs::read(plugin("my_storage")).unwrap();
     let sections = [section::CONTRACT, section::DESCRIPTOR];

@@ -75,7 +75,7 @@ fn slow_a_new_stack_passes_its_tests_and_its_check() {
 }
 
 #[test]
-fn disruption_budgets_follow_the_rule_and_the_weights() {
+fn slow_disruption_budgets_follow_the_rule_and_the_weights() {
     let user = user();
     user.run("plugin install brook.wasm");
     let mut nodes = vec![json!({}); 9];
@@ -87,7 +87,7 @@ fn disruption_budgets_follow_the_rule_and_the_weights() {
 }
 
 #[test]
-fn only_settings_without_effect_are_reported() {
+fn slow_only_settings_without_effect_are_reported() {
     let user = user();
     user.run("plugin install brook.wasm");
     // Setting an option to its default value must not cause the warning.
@@ -107,7 +107,7 @@ fn only_settings_without_effect_are_reported() {
 }
 
 #[test]
-fn a_stack_in_an_index_is_suggested_and_can_be_installed() {
+fn slow_a_stack_in_an_index_is_suggested_and_can_be_installed() {
     let user = user();
     let add = "plugin index add-entry index brook.wasm";
     user.fails(add, 1)

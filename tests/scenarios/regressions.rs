@@ -76,7 +76,7 @@ fn slow_only_apply_rolls_out_the_output_of_a_new_binary() {
 }
 
 #[test]
-fn an_operation_does_not_prune_the_peer_that_a_teammate_adds() {
+fn slow_an_operation_does_not_prune_the_peer_that_a_teammate_adds() {
     let mut world = start("fabric");
     let step = "hold input run identity-issue name=guest org=org1 / apply --peers 3";
     let outcomes = world.step(step).unwrap();
@@ -206,7 +206,7 @@ fn slow_a_killed_backup_from_checkpoints_leaves_no_node_stopped() {
 }
 
 #[test]
-fn a_backup_cleans_up_after_sighup() {
+fn slow_a_backup_cleans_up_after_sighup() {
     let mut world = start("raft");
     world.step(&format!("hangup {COPYING_BACKUP}")).unwrap();
     assert_eq!(world.counts["signal"], 1);
@@ -395,7 +395,7 @@ fn slow_doctor_names_the_stopped_peer_for_which_a_hook_waits() {
 }
 
 #[test]
-fn a_killed_consistent_backup_is_cleaned_up_and_a_complete_one_restores() {
+fn slow_a_killed_consistent_backup_is_cleaned_up_and_a_complete_one_restores() {
     let mut world = start("cita");
     world
         .step("kill 1,after,POST,pod/ backup --consistent")
@@ -428,12 +428,12 @@ fn slow_a_peer_that_is_added_to_a_stopped_chain_joins_its_channel_at_the_start()
 }
 
 #[test]
-fn doctor_fails_while_stopped_peers_prevent_endorsement() {
+fn slow_doctor_fails_while_stopped_peers_prevent_endorsement() {
     replay("fabric", "stop peer0.org1; stop peer1.org1; heal");
 }
 
 #[test]
-fn plans_say_when_they_interrupt_commits() {
+fn slow_plans_say_when_they_interrupt_commits() {
     let mut world = start("fabric");
     assert!(!world.expect("stop peer1.org1", &[0]).contains("interrupts"));
     for step in [

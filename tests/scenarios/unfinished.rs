@@ -9,7 +9,7 @@ use super::world::World;
 const ACTIVATION: &str = "2,before,POST,secret/";
 
 #[test]
-fn a_rotation_protects_the_validator_set_and_its_budget() {
+fn slow_a_rotation_protects_the_validator_set_and_its_budget() {
     let mut world = World::new(Chain::find("goquorum"));
     let old = world.network().lock().unwrap().identities["node1"].clone();
     world.expect("stop node1", &[0]);

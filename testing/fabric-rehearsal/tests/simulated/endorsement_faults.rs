@@ -47,6 +47,6 @@ fn all_steps_stand_every_fault_where_the_orderers_are() {
 }
 
 #[test]
-fn all_steps_stand_every_fault_where_no_orderer_is() {
+fn slow_all_steps_stand_every_fault_where_no_orderer_is() {
     stands(&BY_TWO);
 }

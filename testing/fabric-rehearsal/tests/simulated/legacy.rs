@@ -131,7 +131,7 @@ fn a_chaincode_of_1_4_is_deployed_called_and_upgraded() {
 }
 
 #[test]
-fn a_deployment_stands_every_fault() {
+fn slow_a_deployment_stands_every_fault() {
     let (mut network, start) = joined();
     let mut end = start.clone();
     deploys(&mut network, &mut end, &Faults::none()).unwrap();
@@ -246,7 +246,7 @@ fn an_upgrade_writes_the_version_and_moves_the_chaincode() {
 }
 
 #[test]
-fn an_upgrade_stands_what_is_lost_after_it_was_done() {
+fn slow_an_upgrade_stands_what_is_lost_after_it_was_done() {
     let (mut network, mut start) = joined();
     deploys(&mut network, &mut start, &Faults::none()).unwrap();
     let mut end = start.clone();

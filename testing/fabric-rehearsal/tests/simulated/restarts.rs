@@ -25,7 +25,7 @@ const ORDERER: &str = "orderer/orderer1.orderer";
 const PEER: &str = "peer/peer0.org1";
 
 #[test]
-fn a_gate_stands_every_fault_and_opens_no_sooner_than_the_node_is_back() {
+fn slow_a_gate_stands_every_fault_and_opens_no_sooner_than_the_node_is_back() {
     for (release, kind, orderers) in [
         (Release::V2_5, Orderers::Raft, 3),
         (Release::V3_1, Orderers::Bft, 4),

@@ -69,7 +69,7 @@ fn a_private_contract_is_deployed_once_and_read_by_two() {
 }
 
 #[test]
-fn acceptance_begins_again_and_comes_to_the_same_end() {
+fn slow_acceptance_begins_again_and_comes_to_the_same_end() {
     let what = call("accept", "chain", json!({}));
     let fresh = Network::private(4);
     let mut network = fresh.clone();

@@ -118,7 +118,7 @@ fn the_user_says_whose_peers_are_asked() {
 /// A call that reports success has run exactly once, even after a lost response or a killed process.
 /// After success was reported, the same command starts a new call.
 #[test]
-fn a_call_is_made_once_whatever_is_lost_and_whoever_is_killed() {
+fn slow_a_call_is_made_once_whatever_is_lost_and_whoever_is_killed() {
     for spec in [raft, alone, bft] {
         let (mut network, mut ledger) = brought_up(spec());
         let add = json!({"call": "[\"add\", \"counter\", \"1\"]"});

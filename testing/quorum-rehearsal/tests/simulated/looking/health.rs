@@ -75,7 +75,7 @@ fn nodes_that_do_not_answer_are_an_error_only_without_a_quorum() {
 }
 
 #[test]
-fn long_rounds_after_an_outage_end_when_the_validators_restart_together() {
+fn slow_long_rounds_after_an_outage_end_when_the_validators_restart_together() {
     let mut network = Network::voting("qbft", 5, 4);
     network.silent.extend([node(2), node(3)]);
     (0..40).for_each(|_| network.sleep(1000));
