@@ -22,6 +22,10 @@ jobs:
     # This image includes Go, kubectl, Google Chrome, and conda, which installs the linters.
     runs-on: ubuntu-24.04
     timeout-minutes: 150
+    env:
+      # As in .ci/run, so that the later steps reuse its build.
+      CARGO_INCREMENTAL: 0
+      CARGO_PROFILE_DEV_DEBUG: 0
     steps:
       - uses: actions/checkout@v7
         with:
