@@ -27,6 +27,7 @@ func (r *run) pods(selector string) string {
 func (r *run) subscribe(url, count string) <-chan struct{} {
 	command := exec.CommandContext(r.t.Context(), "node", "contracts/subscribers.mjs", count)
 	command.Env = append(os.Environ(), "ETH_WS_URL="+url)
+	command.Stderr = os.Stderr
 	output, err := command.StdoutPipe()
 	r.check(err)
 	r.check(command.Start())

@@ -4,12 +4,16 @@
 
 import { WebSocketProvider } from 'ethers';
 
-const blocks = [];
+// All connections open first, because each would otherwise wait behind the notifications of the earlier ones.
+const providers = [];
 for (let count = Number(process.argv[2]); count > 0; count--) {
     const provider = new WebSocketProvider(process.env.ETH_WS_URL);
-    provider.websocket.addEventListener('close', () => process.exit(1));
+    provider.websocket.addEventListener('close', ({ code }) => {
+        console.error(`one of ${providers.length} connections closed with code ${code} after ${process.uptime().toFixed()} s`);
+        process.exit(1);
+    });
     await provider.getNetwork();
-    blocks.push(new Promise((resolve) => provider.on('block', resolve)));
+    providers.push(provider);
 }
-await Promise.all(blocks);
+await Promise.all(providers.map((provider) => new Promise((resolve) => provider.on('block', resolve))));
 console.log('subscribed');
