@@ -87,6 +87,19 @@ func renewFabricCertificates(r *run) {
 	if !r.fabric().Expiry.After(expiry) {
 		r.errorf("the user's certificate still expires at %s", expiry)
 	}
+	r.awaitOldIdentitiesForgotten()
+}
+
+// awaitOldIdentitiesForgotten waits until no peer has dialed a replaced certificate for longer than Fabric's default redial interval.
+func (r *run) awaitOldIdentitiesForgotten() {
+	r.await(func() error {
+		for _, pod := range r.cluster.Pods("peer") {
+			if strings.Contains(r.stdout("kubectl", "logs", pod.Name, "-c", "peer", "--since=35s"), "changed its PKI-ID") {
+				return fmt.Errorf("%s still dials the old identity of a peer", pod.Node)
+			}
+		}
+		return nil
+	})
 }
 
 // recoverFromExpiry lets the certificates of all nodes and users expire.

@@ -15,6 +15,15 @@ use crate::options::Options;
 /// With that default, a peer could reconnect late after an outage, by almost half of the outage's duration.
 const LONGEST_RECONNECT_PAUSE: &str = "5s";
 
+/// The pause between a peer's attempts to dial the peers that gossip considers dead.
+/// A peer forgets the old certificate of another peer only when it dials that peer, and each such dial replaces a working connection.
+/// Peers exchange their dead members every 4 seconds. With Fabric's default of 25 seconds, they learn an old certificate from each other
+/// faster than they forget it, so gossip keeps disconnecting after a renewal.
+const GOSSIP_RECONNECT_PAUSE: &str = "1s";
+
+/// How often a new peer dials an unreachable anchor peer. With the dial timeout of 3 seconds, that takes about an hour, as in Fabric.
+const GOSSIP_CONNECTION_ATTEMPTS: &str = "900";
+
 /// The inputs from which a peer's environment is built.
 #[derive(Debug)]
 pub struct Environment<'a> {
@@ -39,9 +48,11 @@ pub struct Environment<'a> {
 }
 
 /// The environment variables that the user may override with the `env` option.
-pub const PRESETS: [&str; 6] = [
+pub const PRESETS: [&str; 8] = [
     "PEER_DELIVERYCLIENT_RECONNECTBACKOFFTHRESHOLD",
+    "PEER_GOSSIP_MAXCONNECTIONATTEMPTS",
     "PEER_GOSSIP_MEMBERSHIPTRACKERINTERVAL",
+    "PEER_GOSSIP_RECONNECTINTERVAL",
     "PEER_KEEPALIVE_CLIENT_TIMEOUT",
     "PEER_KEEPALIVE_DELIVERYCLIENT_INTERVAL",
     "PEER_KEEPALIVE_DELIVERYCLIENT_TIMEOUT",
@@ -88,6 +99,14 @@ impl Environment<'_> {
         set(
             "CORE_PEER_GOSSIP_MEMBERSHIPTRACKERINTERVAL",
             "1s".to_owned(),
+        );
+        set(
+            "CORE_PEER_GOSSIP_RECONNECTINTERVAL",
+            GOSSIP_RECONNECT_PAUSE.to_owned(),
+        );
+        set(
+            "CORE_PEER_GOSSIP_MAXCONNECTIONATTEMPTS",
+            GOSSIP_CONNECTION_ATTEMPTS.to_owned(),
         );
         set(
             "CORE_PEER_DELIVERYCLIENT_RECONNECTBACKOFFTHRESHOLD",

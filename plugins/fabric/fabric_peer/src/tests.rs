@@ -69,6 +69,9 @@ fn the_environment_of_2_5_and_3_1_is_complete() {
         "CORE_PEER_CHAINCODELISTENADDRESS=127.0.0.1:7052",
         "CORE_PEER_GOSSIP_BOOTSTRAP=peer1.org1:7051",
         "CORE_PEER_GOSSIP_EXTERNALENDPOINT=peer0.org1:7051",
+        // Peers must forget a replaced certificate before they exchange their dead members again.
+        "CORE_PEER_GOSSIP_RECONNECTINTERVAL=1s",
+        "CORE_PEER_GOSSIP_MAXCONNECTIONATTEMPTS=900",
         // These settings make block delivery resume quickly, even after a long outage of all orderers.
         "CORE_PEER_GOSSIP_MEMBERSHIPTRACKERINTERVAL=1s",
         "CORE_PEER_DELIVERYCLIENT_RECONNECTBACKOFFTHRESHOLD=5s",

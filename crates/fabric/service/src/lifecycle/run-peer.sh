@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Succeeds when a channel has spent 30 seconds waiting for private data, and little of that time in commits. Prints the names and
 # heights of such channels. Fails once the peer has been up to date for two minutes.
-# A shorter wait would be too early, because gossip redials another peer after 25 seconds.
+# A shorter wait would be too early, because another party's peers may redial only every 25 seconds, which is Fabric's default.
 # The state has one line for each waiting channel: name, height, seconds spent in commits, and number of readings.
 await_stall() {
   state='' calm=0

@@ -45,8 +45,8 @@ const REPORT_AFTER_MS: u64 = 10_000;
 const PAUSES_MS: (u32, u32) = (200, 500);
 /// How often the certificates of the other nodes are checked during a wait, in milliseconds.
 const EXPIRY_CHECK_EVERY_MS: u64 = 5_000;
-/// How long a peer that has all blocks waits for gossip, in milliseconds. Peers retry a lost connection every 25 seconds, and
-/// update the metric at least every 5 seconds.
+/// How long a peer that has all blocks waits for gossip, in milliseconds. With Fabric's defaults, peers retry a lost connection
+/// every 25 seconds, and update the metric every 5 seconds.
 const GOSSIP_WAIT_MS: u64 = 35_000;
 /// How long to wait for peers to reconnect to a restarted BFT orderer, in milliseconds.
 /// A peer's Gateway must reach a quorum of the orderers. The wait is fixed, because no metric shows the Gateway's connections.
