@@ -5,6 +5,8 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
+use chain_cluster::ConnectFlags;
+use chain_cluster::forward::{HttpRequest, PodPort};
 use chain_rehearsal::TextAssertions as _;
 
 use super::*;
@@ -196,4 +198,47 @@ async fn a_proxy_that_allows_only_websockets_still_forwards() {
     let forward = Listening::forward(&filtered, 8545);
     assert_echoes(&mut forward.connect());
     refused.try_recv().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_closed_port_is_recognized_through_a_distant_api_server() {
+    let user = echoing_chain("tunnel-distant").await;
+    let to = PodPort {
+        namespace: user.admin.namespace.clone(),
+        pod: "demo-node0-0".to_owned(),
+        port: 8545,
+    };
+    // The first connection ends without the kubelet's message, as it does when that message is lost. The port is then closed.
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let pod = plane().pods_folder().join(&to.namespace).join(&to.pod);
+    let (file, port) = (pod.join("ports/8545"), server.local_addr().unwrap().port());
+    std::fs::write(&file, port.to_string()).unwrap();
+    std::thread::spawn(move || {
+        let (mut stream, _) = server.accept().unwrap();
+        std::fs::remove_file(file).unwrap();
+        stream.shutdown(Shutdown::Write).unwrap();
+        std::io::copy(&mut stream, &mut std::io::sink())
+    });
+    let delay = Handshake::Delay(Duration::from_secs(2));
+    let relay = Relay::start(&user.admin.server, delay).await;
+    let distant = user.through(&format!("https://127.0.0.1:{}", relay.port));
+    let flags = ConnectFlags {
+        kubeconfig: Some(distant.kubeconfig.clone()),
+        ..ConnectFlags::default()
+    };
+    let request = HttpRequest {
+        h2: false,
+        tls: None,
+        method: "GET".to_owned(),
+        path: "/".to_owned(),
+        headers: Vec::new(),
+        body: Vec::new(),
+        timeout: Duration::from_mins(1),
+    };
+    let connection = Connection::open(&flags).await.unwrap();
+    let error = connection.pod_request(&to, &request).await.unwrap_err();
+    assert_eq!(
+        error.to_string(),
+        "nothing is listening on port 8545: connection refused"
+    );
 }

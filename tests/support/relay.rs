@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -11,8 +12,12 @@ use tokio::sync::watch;
 #[derive(Clone, Copy)]
 pub enum Handshake {
     None,
+    /// No handshake, but a wait, as for a distant server.
+    Delay(Duration),
     HttpConnect,
-    Socks { needs_password: bool },
+    Socks {
+        needs_password: bool,
+    },
 }
 
 pub struct Relay {
@@ -71,6 +76,10 @@ impl Relay {
 async fn accept(client: &mut TcpStream, handshake: Handshake) -> io::Result<String> {
     match handshake {
         Handshake::None => Ok(String::new()),
+        Handshake::Delay(time) => {
+            tokio::time::sleep(time).await;
+            Ok(String::new())
+        }
         Handshake::HttpConnect => {
             let mut request = String::new();
             while !request.ends_with("\r\n\r\n") {

@@ -123,7 +123,9 @@ impl crate::Connection {
         let answer = self.pod_connections.request(&self.client, to, request);
         match answer.await {
             Err(error @ (ForwardError::Http(_) | ForwardError::Handshake(_))) => {
-                Err(refused_port(&self.client, to).await.unwrap_or(error))
+                let refused = refused_port(&self.client, to);
+                let refused = tokio::time::timeout(request.timeout, refused).await;
+                Err(refused.ok().flatten().unwrap_or(error))
             }
             answer => answer,
         }
@@ -145,12 +147,9 @@ impl crate::Connection {
 /// Checks whether a process listens on the port, and returns an error if none does. The kubelet reports a closed port, but its message can
 /// be lost once data has been written to the stream. This function therefore opens a new connection and writes nothing to it.
 async fn refused_port(client: &kube::Client, to: &PodPort) -> Option<ForwardError> {
-    let told = async {
-        let mut idle = ForwardStream::open(client, to).await.ok()?;
-        idle.take_kubelet_error()?.await
-    };
-    // If a process is listening, the kubelet sends no message and this times out.
-    let message = tokio::time::timeout(Duration::from_secs(1), told);
+    let mut idle = ForwardStream::open(client, to).await.ok()?;
+    // If a process is listening, the kubelet sends no message and this times out. Opening the stream can take longer than this wait.
+    let message = tokio::time::timeout(Duration::from_secs(1), idle.take_kubelet_error()?);
     Some(ForwardError::Port {
         port: to.port,
         pod: to.pod.clone(),
