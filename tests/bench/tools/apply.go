@@ -34,6 +34,16 @@ func (b bench) besideApply(work string, rounds int, line string) figure {
 	return timed(work, ours, "`apply`", theirs)
 }
 
+// addedByLatency measures how much longer a command takes through a slow connection. A ratio to `kubectl apply`
+// would rise on a slower computer, because kubectl mostly waits for the network and `create` for the CPU.
+func (b bench) addedByLatency(work, line string) figure {
+	creating := func(through bench) func() sample {
+		return func() sample { return through.run(line + b.inNewNamespace()) }
+	}
+	far, near := inTurn(7, creating(b.delayed()), creating(b))
+	return figure{work: work, value: far.ms - near.ms, unit: "ms", limit: 550}
+}
+
 func apply(b bench) []figure {
 	b = b.withPlane()
 	defer b.stopPlane()
@@ -45,7 +55,7 @@ func apply(b bench) []figure {
 	ours, theirs := inTurn(3, b.running("chain diff bench"), b.running("kubectl diff --server-side --force-conflicts -f objects.yaml"))
 	return []figure{
 		b.besideApply("`create` of 400 objects", 3, line),
-		b.delayed().besideApply("`create` of 400 objects, 20 ms latency", 3, line),
+		b.addedByLatency("`create` of 400 objects: time added by 20 ms latency", line),
 		timed("`diff` of 400 objects", ours, "`diff`", theirs),
 	}
 }
