@@ -24,10 +24,15 @@ func (b bench) inNewNamespace() string {
 	return " -n " + name
 }
 
+// creating returns a function that runs the command in a new namespace, for inTurn.
+func (b bench) creating(line string) func() sample {
+	return func() sample { return b.run(line + b.inNewNamespace()) }
+}
+
 // besideApply compares creating a chain with `kubectl apply` of the same objects, which are rendered
 // in advance.
 func (b bench) besideApply(work string, rounds int, line string) figure {
-	ours, theirs := inTurn(rounds, func() sample { return b.run(line + b.inNewNamespace()) }, func() sample {
+	ours, theirs := inTurn(rounds, b.creating(line), func() sample {
 		b.save(line + b.inNewNamespace())
 		return b.run("kubectl apply --server-side -f objects.yaml")
 	})
@@ -37,10 +42,7 @@ func (b bench) besideApply(work string, rounds int, line string) figure {
 // addedByLatency measures how much longer a command takes through a slow connection. A ratio to `kubectl apply`
 // would rise on a slower computer, because kubectl mostly waits for the network and `create` for the CPU.
 func (b bench) addedByLatency(work, line string) figure {
-	creating := func(through bench) func() sample {
-		return func() sample { return through.run(line + b.inNewNamespace()) }
-	}
-	far, near := inTurn(7, creating(b.delayed()), creating(b))
+	far, near := inTurn(7, b.delayed().creating(line), b.creating(line))
 	return figure{work: work, value: far.ms - near.ms, unit: "ms", limit: 550}
 }
 
@@ -66,10 +68,8 @@ func addon(b bench) []figure {
 	defer b.stopPlane()
 	b.restControllers()
 	check(os.Symlink(must(filepath.Abs("sample-plugins/gateway")), filepath.Join(b.work, "gateway")))
-	create := func(flags string) func() sample {
-		return func() sample { return b.run(createChain + "--stack evm --nodes 50" + flags + b.inNewNamespace()) }
-	}
-	with, without := inTurn(5, create(" --addon ./gateway --grant gateway=connect"), create(""))
+	const line = createChain + "--stack evm --nodes 50"
+	with, without := inTurn(5, b.creating(line+" --addon ./gateway --grant gateway=connect"), b.creating(line))
 	return []figure{timed("`create` of 50 Besu nodes with an add-on", with, "no add-on", without)}
 }
 
