@@ -192,7 +192,7 @@ func fabricSpec(release, version string, s settings) object {
 }
 
 var (
-	fabricRenewal = scenario{name: "renew-certificates", steps: renewFabricCertificates}
+	fabricRenewal = scenario{name: "renew-certificates", steps: renewNewFabricCertificates}
 	fabricExpiry  = scenario{name: "expired-certificates", steps: recoverFromExpiry, initial: &settings{certificateValidity: 2 * time.Minute}}
 )
 

@@ -80,6 +80,12 @@ func renewCertificates(r *run) {
 	r.expectReplaced(false, func() { r.must("run", "cert-renew", "--chain", chainName) })
 }
 
+// renewNewFabricCertificates first waits for a minute, because the dates of certificates are rounded to the minute.
+func renewNewFabricCertificates(r *run) {
+	r.sleep(time.Minute)
+	renewFabricCertificates(r)
+}
+
 func renewFabricCertificates(r *run) {
 	expiry := r.fabric().Expiry
 	renewCertificates(r)
