@@ -45,6 +45,8 @@ pub struct Environment<'a> {
     pub options: &'a Options,
     /// Whether this chain configures all orderers of its channels. See [`owns_all_orderers`].
     pub owns_all_orderers: bool,
+    /// Whether other tools manage some nodes. See [`has_imported_channel`].
+    pub has_imported_channel: bool,
 }
 
 /// The environment variables that the user may override with the `env` option.
@@ -62,12 +64,17 @@ pub const PRESETS: [&str; 8] = [
 /// Whether this chain configures all orderers of its channels.
 /// Only then may peers send frequent keepalives: by default, an orderer disconnects a peer that sends more than one per minute.
 pub fn owns_all_orderers(network: &Network) -> bool {
-    let is_imported =
-        |channel| extra::of::<extra::Channel>(channel).is_ok_and(|about| about.block.is_some());
     !network
         .of_kind(kind::ORDERER)
         .any(|orderer| orderer.foreign)
-        && !network.of_kind(kind::CHANNEL).any(is_imported)
+        && !has_imported_channel(network)
+}
+
+/// Whether other tools manage some nodes of a channel. Those nodes probably have Fabric's default settings.
+pub fn has_imported_channel(network: &Network) -> bool {
+    network.of_kind(kind::CHANNEL).any(|channel| {
+        extra::of::<extra::Channel>(channel).is_ok_and(|about| about.block.is_some())
+    })
 }
 
 impl Environment<'_> {
@@ -100,14 +107,17 @@ impl Environment<'_> {
             "CORE_PEER_GOSSIP_MEMBERSHIPTRACKERINTERVAL",
             "1s".to_owned(),
         );
-        set(
-            "CORE_PEER_GOSSIP_RECONNECTINTERVAL",
-            GOSSIP_RECONNECT_PAUSE.to_owned(),
-        );
-        set(
-            "CORE_PEER_GOSSIP_MAXCONNECTIONATTEMPTS",
-            GOSSIP_CONNECTION_ATTEMPTS.to_owned(),
-        );
+        // Peers with Fabric's default keep passing on old certificates. Beside them, a shorter pause only replaces more connections.
+        if !self.has_imported_channel {
+            set(
+                "CORE_PEER_GOSSIP_RECONNECTINTERVAL",
+                GOSSIP_RECONNECT_PAUSE.to_owned(),
+            );
+            set(
+                "CORE_PEER_GOSSIP_MAXCONNECTIONATTEMPTS",
+                GOSSIP_CONNECTION_ATTEMPTS.to_owned(),
+            );
+        }
         set(
             "CORE_PEER_DELIVERYCLIENT_RECONNECTBACKOFFTHRESHOLD",
             LONGEST_RECONNECT_PAUSE.to_owned(),

@@ -59,6 +59,7 @@ pub struct Peer {
     network: Network,
     overrides: ChannelOverrides,
     owns_all_orderers: bool,
+    has_imported_channel: bool,
 }
 
 impl Plugin for Peer {
@@ -126,6 +127,7 @@ impl Plugin for Peer {
         let network = Network::new(topology)?;
         Ok(Self {
             owns_all_orderers: environment::owns_all_orderers(&network),
+            has_imported_channel: environment::has_imported_channel(&network),
             network,
             overrides: ChannelOverrides::default(),
         })
@@ -150,6 +152,7 @@ impl Plugin for Peer {
             runtime: &runtime,
             options: &options,
             owns_all_orderers: self.owns_all_orderers,
+            has_imported_channel: self.has_imported_channel,
         };
         let without_docker = runtime.without_docker(network.release);
         let overrides = self.overrides.of(at, network, &org.id)?;

@@ -107,6 +107,31 @@ fn the_environment_of_2_5_and_3_1_is_complete() {
 }
 
 #[test]
+fn peers_of_an_imported_channel_redial_at_fabrics_default_rate() {
+    let mut topology = topology(Release::V2_5, 2);
+    let mut subjects = topology.subjects.iter_mut();
+    let channel = subjects.find(|subject| subject.kind == kind::CHANNEL);
+    let channel = channel.unwrap();
+    let mut extra: Value = serde_json::from_str(&channel.extra).unwrap();
+    extra["block"] = json!("");
+    channel.extra = extra.to_string();
+    let host = runs(&json!({"kind": "ccaas"}));
+    let imported = rendered(topology, &host, &json!({})).unwrap();
+    let imported = fixture::variables(&imported, CONTAINER);
+    let mut omitted = fixture::variables(&usual(Release::V2_5), CONTAINER);
+    omitted.retain(|variable| !has(&imported, variable));
+    omitted.sort();
+    assert_eq!(
+        omitted,
+        [
+            "CORE_PEER_GOSSIP_MAXCONNECTIONATTEMPTS=900",
+            "CORE_PEER_GOSSIP_RECONNECTINTERVAL=1s",
+            "CORE_PEER_KEEPALIVE_DELIVERYCLIENT_INTERVAL=10s",
+        ]
+    );
+}
+
+#[test]
 fn its_files_lie_where_it_looks_for_them() {
     let rendered = usual(Release::V2_5);
     assert_eq!(
